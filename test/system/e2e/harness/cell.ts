@@ -196,7 +196,7 @@ export class LiveCell extends CellNodes implements AsyncDisposable {
     const isCommitted = async (): Promise<boolean> => {
       if ((await this.progress()).lag > 0) return false;
       seconds = (performance.now() - began) / 1_000; // without the time to read `<topic>.later`
-      return !(await this.hasOpenMoves());
+      return !(await this.hasDivertedTasks());
     };
     await this.waitFor("every task to be committed", isCommitted, timeoutMs);
     await Bun.sleep(LOG_LAG_MS); // the log lines of a task can come after its commit
@@ -211,7 +211,7 @@ export class LiveCell extends CellNodes implements AsyncDisposable {
       const cores = [...(await this.cores()).values()];
       const answer = cores.length >= (this.options.supervise ? this.nodes.length : 1);
       const isCalm = answer && cores.every(({ inFlight, doubtful }) => inFlight === 0 && doubtful === 0);
-      return isCalm && !(await this.hasOpenMoves());
+      return isCalm && !(await this.hasDivertedTasks());
     };
     await this.waitFor("every record committed, nothing in flight, no doubts", isSettled, timeoutMs);
   }

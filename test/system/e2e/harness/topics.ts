@@ -20,7 +20,8 @@ const ANSWER_MS = 30_000;
 
 type SideTopic = "dead" | "parked" | "later";
 
-function isMove({ headers }: FoundRecord): boolean {
+/** Whether a task is in `<topic>.later` to move to an idle node (R35), or to wait for its check after a crash. */
+function isDiverted({ headers }: FoundRecord): boolean {
   const awaitsCheck = headers[DeadLetterHeader.reason] === "later-unclear" && !headers[DeadLetterHeader.error];
   return awaitsCheck || WAITING_SINCE_HEADER in headers;
 }
@@ -253,11 +254,8 @@ export class CellTopics {
     };
   }
 
-  /**
-   * Whether tasks are not committed yet in `<topic>.later` that are there through no failure or delay of their own: they
-   * have moved to an idle node (R35), or wait for their check after a crash. Their originals are committed.
-   */
-  async hasOpenMoves(): Promise<boolean> {
+  /** Whether a diverted task is not committed yet. The task topic does not show it: its original is committed. */
+  async hasDivertedTasks(): Promise<boolean> {
     for (const topic of this.topics) {
       if ((await this.written("later", topic)) === 0) continue;
       // The commits are read first, because a task that moves on is written before its last record is committed.
@@ -271,7 +269,7 @@ export class CellTopics {
         record.partition === WAITING_PARTITION
           ? !deleted.has(keyOf(record))
           : record.offset >= committed.get(record.partition)!;
-      if (records.some((record) => isMove(record) && isOpen(record))) return true;
+      if (records.some((record) => isDiverted(record) && isOpen(record))) return true;
     }
     return false;
   }

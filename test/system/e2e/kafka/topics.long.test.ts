@@ -170,7 +170,7 @@ test("a power cut takes the log's end and the group's offsets: the partition sto
     ]);
 
     await Promise.all(cell.nodes.map((node) => node.restart()));
-    const isDone = async () => (await cell.offsets())[1]?.committed === 20 && !(await cell.hasOpenMoves());
+    const isDone = async () => (await cell.offsets())[1]?.committed === 20 && !(await cell.hasDivertedTasks());
     await cell.waitFor("the other partition", isDone);
     const why = "this cell has read offsets up to 60, and the record at 10 was written after that";
     const text = await untilStopped(cell, [0], `the log lost its end (${why})`);

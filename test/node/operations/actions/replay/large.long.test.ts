@@ -20,13 +20,14 @@ test("a replay of 200,000 tasks shows its progress, and its node keeps its lease
     for (let from = 0; from < TASKS; from += 5_000) await cell.send(all.slice(from, from + 5_000));
   });
   const url = `http://${addressOf(node!)}`;
+  const metrics = async (): Promise<string> => (await fetch(`${url}/metrics`)).text();
   const metric = async (name: string): Promise<number> =>
-    Number(new RegExp(`^${name}\\S* (\\S+)`, "m").exec(await (await fetch(`${url}/metrics`)).text())![1]);
+    Number(new RegExp(`^${name}\\S* (\\S+)`, "m").exec(await metrics())![1]);
   // The check has found none of those tasks. So a replay is refused until it has found one that the fix has paid.
   let good = 0;
   await cell.waitFor("the end of the alarm", async () => {
     await cell.send(paymentsOf(`good-${good++}`, 1));
-    return !/check-misses".* 1$/m.test(await (await fetch(`${url}/metrics`)).text());
+    return !/check-misses".* 1$/m.test(await metrics());
   });
   await cell.settled();
   const bytesBefore = await metric("process_resident_memory_bytes");
