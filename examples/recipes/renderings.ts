@@ -1,4 +1,4 @@
-// Before you copy this, read docs/tasks/recipes.md#a-worker
+// Before you copy this, read docs/tasks/recipes.md#a-worker-thread
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { defineTasks, NothingHappened } from "vouch";

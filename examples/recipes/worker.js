@@ -1,4 +1,4 @@
-// Before you copy this, read docs/tasks/recipes.md#a-worker
+// Before you copy this, read docs/tasks/recipes.md#a-worker-thread
 import { parentPort, workerData } from "node:worker_threads";
 import { isPrinterBusy, renderAndPrint } from "./printer.js";
 

@@ -1,4 +1,4 @@
-/** Runs the recipes "A script" and "A Worker" of examples/recipes, and counts their effects. */
+/** Runs the recipes "A script" and "A worker thread" of examples/recipes, and counts their effects. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { recipe } from "../../project/docs/recipes.ts";
