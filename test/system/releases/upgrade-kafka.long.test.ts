@@ -125,7 +125,9 @@ test.concurrent.each(COORDINATORS)(
       const ending = topics.filter(({ topic }) => !/-(paused|ordered)$/.test(topic));
       return ending.every(({ tasks }) => tasks.executed + tasks.parked === tasks.total);
     });
-    expect(cell.output().match(/.*(unreadable|is not a \w+'s record|was not accepted).*/g)).toBeNull();
+    // In a rollback, the older node's link is put off until the delayed tasks that were moved early are due.
+    const complaints = cell.output().match(/.*(unreadable|is not a \w+'s record|was not accepted).*/g) ?? [];
+    expect(complaints.filter((line) => !line.includes("an older release joins in a second"))).toEqual([]);
     await cell.stop("SIGTERM");
     const letters = await readTopicOf(cell.log, `${cell.name}-unchecked.parked`);
     const parked = letters.map(({ value }) => JSON.parse(Buffer.from(value!).toString()).name);

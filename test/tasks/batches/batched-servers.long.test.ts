@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { startInserts } from "../../../bench/batched/inserts.ts";
 import { openStage } from "../../../bench/harness/stage.ts";
-import { fillTopic } from "../../../bench/harness/topic.ts";
+import { BENCH_TOPIC, fillTopic } from "../../../bench/harness/topic.ts";
+import { WAITING_PARTITION } from "../../../src/tasks/records/later.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 
 test("100,000 rows go into PostgreSQL in batches through the kill of a node, each once", async () => {
@@ -16,11 +17,21 @@ test("100,000 rows go into PostgreSQL in batches through the kill of a node, eac
   await crew.until("a node is in full swing", () => busy() >= 0);
   process.kill(crew.pids[busy()]!, "SIGKILL");
   expect(crew.handled).toBeLessThan(tasks);
-  await waitUntil("all tasks to be committed", () => cell.isSettled(), 300_000, 500);
 
   // The rows of one insert have the same `xmin`.
-  const [found] =
-    await sql`SELECT count(*)::int AS rows, count(DISTINCT n)::int AS tasks, count(DISTINCT xmin::text)::int AS inserts FROM effects`;
+  const count = async () =>
+    (
+      await sql`SELECT count(*)::int AS rows, count(DISTINCT n)::int AS tasks, count(DISTINCT xmin::text)::int AS inserts FROM effects`
+    )[0];
+  // The interrupted tasks are committed in their topic, and wait for their check in `.later`.
+  await waitUntil("a row for each task", async () => (await count()).tasks === tasks, 300_000, 500);
+  const isLaterCommitted = async () =>
+    (await stage.admin.groupOffsets("inserts", `${BENCH_TOPIC}.later`)).every(
+      ({ partition, committed, logEnd }) => partition === WAITING_PARTITION || (committed ?? 0) === logEnd,
+    );
+  await waitUntil("the last commits", async () => (await cell.isSettled()) && isLaterCommitted(), 60_000, 500);
+
+  const found = await count();
   expect(found).toMatchObject({ rows: tasks, tasks });
   expect(found.inserts).toBeLessThan(tasks / 10);
 }, 600_000);

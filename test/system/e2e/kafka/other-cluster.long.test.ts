@@ -38,7 +38,7 @@ test.each(["zookeeper", "kafka"] as const)(
 
     await using admin = await adminOf({ kafka: next });
     for (const topic of coordinator === "kafka" ? ["orders"] : ["orders", "vouch.journal"]) {
-      await createTopics(admin, [{ topic, numPartitions: 1 }]);
+      await (topic === "orders" ? createTaskTopics : createTopics)(admin, [{ topic, numPartitions: 1 }]);
       await writeRecords(next, topic, (await readRecords(former, topic)).slice(topic === "orders" ? EXPIRED : 0), true);
     }
     await admin.setOffsets({ groupId: "vouch", topic: "orders", partitions: await admin.fetchTopicOffsets("orders") });
