@@ -211,9 +211,11 @@ test("the recipe for several steps passes", async () => {
     hostname: "127.0.0.1",
     port: 0,
     async fetch(request) {
-      const path = decodeURIComponent(new URL(request.url).pathname);
-      if (request.method === "POST") done.add(`${path}/${((await request.json()) as { reference: string }).reference}`);
-      return new Response(null, { status: request.method === "POST" || done.has(path) ? 200 : 404 });
+      const { pathname, searchParams } = new URL(request.url);
+      if (request.method === "POST")
+        done.add(`${pathname}/${((await request.json()) as { reference: string }).reference}`);
+      const reference = searchParams.get("reference");
+      return Response.json(done.has(`${pathname}/${reference}`) ? [{ reference }] : []);
     },
   });
   const files = { "orders.ts": recipe("several-steps.ts") };
