@@ -227,7 +227,9 @@ export class Payment {
     this.note({ type: "cancel" });
     const { state, text } = await this.#shop.act({ action: "cancel-waiting", key, ...all });
     this.note(`  ${text}`);
-    if (state === "done") this.note({ type: "promise", sends });
+    // A command for the whole topic can have come during the call.
+    const covered = all ? sends : sends.filter((send) => this.#undelayed.includes(send));
+    if (state === "done") this.note({ type: "promise", sends: covered });
   }
 
   async #reschedule(delayMs: number): Promise<string> {
