@@ -3,7 +3,7 @@
  * A call that does not fit gets a 429, whose `Retry-After` says when the next minute begins.
  */
 import { batched } from "../../../../src/tasks/batches/batched.ts";
-import type { Task } from "../../../../src/tasks/definition/define.ts";
+import type { Task, TaskContext } from "../../../../src/tasks/definition/define.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell, PARTITIONS } from "./default-cell.ts";
 import { type Cost, Tally } from "./tally.ts";
@@ -24,24 +24,30 @@ export interface Quota {
   readonly options?: object;
 }
 
-export function playQuota(quota: Quota): Cost {
+export function playQuota(quota: Quota): Cost & { readonly refusals: number } {
   const { hasCheck, keys, tasks = 5_000, rows = 1_000, windowMs = 60_000, nodes, isBulk = true, options } = quota;
   const tally = new Tally();
   const rowsByWindow: number[] = [];
+  let refusals = 0;
   let readClock = (): number => 0;
+  let currentProcess = (): unknown => null;
   const request = async (call: readonly Task<unknown>[]): Promise<void> => {
     tally.requests++;
     await Bun.sleep(REQUEST_MS);
     const window = Math.floor(readClock() / windowMs);
     const used = (rowsByWindow[window] ?? 0) + call.length;
     if (used > rows) {
+      refusals++;
       const headers = { "retry-after": String(Math.ceil(((window + 1) * windowMs - readClock()) / 1_000)) };
       throw new Error("over the quota", { cause: new Response(null, { status: 429, headers }) });
     }
     rowsByWindow[window] = used;
     tally.addEffects(call, { isConfirmed: true });
   };
-  const execute = isBulk ? batched(request) : (task: Task<unknown>) => request([task]);
+  // Simulated nodes share the definition, but each real process has a `batched` of its own.
+  const batchers = new Map<unknown, ReturnType<typeof batched>>();
+  const execute = (task: Task<unknown>, context: TaskContext): Promise<void> =>
+    isBulk ? batchers.getOrInsertComputed(currentProcess(), () => batched(request))(task, context) : request([task]);
   const definition = {
     topic: FIRST_TOPIC,
     onUnknown: "park",
@@ -52,10 +58,11 @@ export function playQuota(quota: Quota): Cost {
   return inDefaultCell({ definitions: [{ ...definition, ...options }], nodes }, (cell) => {
     const sentAt = cell.now;
     readClock = () => cell.now - sentAt;
+    currentProcess = () => cell.time.current;
     for (let i = 0; i < tasks; i++) {
       if (keys === 0) cell.produce(i % PARTITIONS, `row-${i}`, i);
       else cell.produce((i % keys) % PARTITIONS, `row-${i}`, i, { key: `customer-${i % keys}` });
     }
-    return { ...tally.finish(cell, tasks, sentAt, (3 * windowMs * tasks) / rows), healthyWait: 0 };
+    return { ...tally.finish(cell, tasks, sentAt, (3 * windowMs * tasks) / rows), healthyWait: 0, refusals };
   });
 }

@@ -13,7 +13,9 @@ beforeAll(loadKeyHash);
 test("three nodes share a quota: each has about one refused call a minute [long]", () => {
   const cost = playQuota({ hasCheck: true, keys: 200, nodes: 3 });
   expect(cost).toMatchObject({ dead: 0, parked: 0, waiting: 0, effects: 1 });
-  expect(cost.requests).toBeLessThanOrEqual(81);
+  // The 5,000 rows use up the quota five times, and fit into 50 full calls.
+  expect(cost.refusals).toBeLessThanOrEqual(3 * 5);
+  expect(cost.requests).toBeLessThan(2 * 50);
 });
 
 test.each([
