@@ -9121,12 +9121,13 @@ function parseRuns(headers) {
   if (!/^\d{1,9}(,\d{1,9})+$/.test(text))
     return null;
   const numbers = text.split(",").map(Number);
-  const [, , , aborted = 0, , afterUnknown = 0, suspicious = 0] = numbers;
+  const [, , , aborted = 0, , afterUnknown = 0, suspicious = 0, requeues = 0] = numbers;
   return {
     ...unpackRuns(numbers),
     ...aborted > 0 && { aborted },
     ...afterUnknown > 0 && { afterUnknown },
-    ...suspicious > 0 && { suspicious }
+    ...suspicious > 0 && { suspicious },
+    ...requeues > 0 && { requeues }
   };
 }
 function parseDueTime(record, group) {

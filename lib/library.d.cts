@@ -2111,6 +2111,8 @@ export declare interface Runs {
     readonly afterUnknown?: number;
     /** 1 while the task waits in `<topic>.later` after a crash that it may have caused. The journal does not get it. */
     readonly suspicious?: number;
+    /** With `coalesce`: how often a snooze has moved the task from `<topic>.later` back into it. Not in the journal. */
+    readonly requeues?: number;
 }
 
 /**

@@ -88,6 +88,33 @@ test.each([false, true])("nor does a second record of a task that has died; afte
   });
 });
 
+test.each([
+  ["has died", () => new FailedForGood("no")],
+  ["waits for its retry", () => new NothingHappened("no")],
+])("nor does the run after a snooze and a restart, if a second record of its task %s", (_, error) => {
+  const definition = () => ({ retry: { attempts: 2, delaysMs: [600_000] } });
+  withDocuments({ definition }, async (documents) => {
+    const { cell } = documents;
+    const id = generateId(FIRST_TOPIC);
+    const steps = severalSteps(documents, error);
+    documents.handler = (task) => {
+      if (task.payload === 0) return Bun.sleep(15_000);
+      return documents.runs.length === 1 ? Promise.reject(new Snooze(30_000)) : steps(task);
+    };
+    // With another payload, the second record does not wait for the snooze.
+    for (const payload of [1, 2]) cell.produce(0, id, payload, { key: "doc" });
+    cell.time.after(5_000, () => cell.drain("a"));
+    cell.time.after(10_000, () => cell.start("a"));
+    await Bun.sleep(20_000);
+    cell.produce(0, null, 0, { key: "doc" }); // holds the key until the snoozed task and the next are granted
+    await Bun.sleep(12_000);
+    documents.versions.set("doc", 1);
+    cell.produce(0, null, 1, { key: "doc" });
+    await Bun.sleep(60_000);
+    expect(documents.indexed).toEqual(documents.versions);
+  });
+});
+
 test("a retry covers what was sent before its first attempt", () => {
   withDocuments({ definition: () => RETRY_FIRST }, async (documents) => {
     documents.handler = (_, { attempt }) => attempt === 1 && Promise.reject(new NothingHappened("no"));

@@ -3,6 +3,7 @@
  * that, because it has the records (`src/node/coalescing`). This file decides when to ask, and tells the runtime
  * which runs are repeats.
  */
+import { MOVE_ROWS_MAX } from "../../../journal/id-segment.ts";
 import { isLater, type PartitionId } from "../../../protocol/identity.ts";
 import type { FirstRun } from "../../../protocol/rows.ts";
 import { hasEndedElsewhere } from "../../ended-elsewhere.ts";
@@ -66,12 +67,14 @@ export function mayBeRepeat(state: SharedState, partition: PartitionState, offse
   // A run on a former owner may have failed without using an attempt.
   if (waits.wasTried(offset) || doubts.has(offset) || partition.assignment.wasReserved(offset)) return true;
   const runs = waits.runs.get(offset);
-  if (runs !== undefined) return Object.values(runs).some((count) => count > 0);
+  if (runs !== undefined && Object.values({ ...runs, requeues: 0 }).some((count) => count > 0)) return true;
   if (!partition.hasId(offset)) return false;
-  // Another record with its id may have failed. A record that has moved has one row of its own.
+  // Another record with its id may have failed, also while this one snoozed. Each move of this one has a row too, and
+  // a full index cannot show a further one.
+  const ownRows = isLater(partition.partitionId) ? Math.min(1 + (runs?.requeues ?? 0), MOVE_ROWS_MAX - 1) : 0;
   const slot = partition.slot(offset);
   const rows = state.ids.find(partition.hashes[2 * slot]!, partition.hashes[2 * slot + 1]!);
-  return rows.length > (isLater(partition.partitionId) ? 1 : 0);
+  return rows.length > ownRows;
 }
 
 /** Whether the handler of a task that runs may have been called before, also if that call has snoozed. */
