@@ -213,7 +213,7 @@ export const LONG: Suite = [
       },
       onKafka("kafka-3.9", "3.9.1"),
       onKafka("kafka-4.4", "4.4.0"),
-      script("images", 20, "test/project/image/main.ts"),
+      script("images", 30, "test/project/image/main.ts"),
       {
         name: "speed",
         argv: TEST,
