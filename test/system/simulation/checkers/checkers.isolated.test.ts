@@ -382,6 +382,13 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.given(0, a, isBad ? FREE_FLAG : 0);
     bench.message(a, answerOf("absent"));
   },
+  "I21: an entry is freed although neither of two answers gives the task back": (bench, isBad) => {
+    const [a] = bench.cell();
+    bench.tick(a);
+    bench.given(0, a, FREE_FLAG);
+    const first = answerOf(isBad ? "running" : "refused");
+    bench.message(a, { ...first, items: [...first.items, ...answerOf("absent").items] });
+  },
   "I22: a task is checked while it runs": (bench, isBad) => {
     const [a, b] = bench.pair();
     bench.produce("");

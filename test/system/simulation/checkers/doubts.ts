@@ -45,9 +45,10 @@ function takenBack(state: MemberState, partitionId: PartitionId, offset: number)
   );
 }
 
-/** One message can answer a question and a revoke about the same task. The later answer counts. */
+/** One message can answer two questions about the same task. The later answer counts, unless it states nothing. */
 function lastStatus(items: readonly AnswerItem[], partitionId: PartitionId, offset: number): AnswerItem["status"] {
-  return items.findLast((item) => item.partitionId === partitionId && item.offset === offset)!.status;
+  const answers = items.filter((item) => item.partitionId === partitionId && item.offset === offset);
+  return answers.findLast(({ status }) => status !== "absent")?.status ?? "absent";
 }
 
 /**
