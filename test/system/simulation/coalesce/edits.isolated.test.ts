@@ -89,17 +89,19 @@ test.each([false, true])("nor does a second record of a task that has died; afte
 });
 
 test.each([
-  ["has died", () => new FailedForGood("no")],
-  ["waits for its retry", () => new NothingHappened("no")],
-])("nor does the run after a snooze and a restart, if a second record of its task %s", (_, error) => {
+  ["a snooze", "has died", [30_000], () => new FailedForGood("no")],
+  ["a snooze", "waits for its retry", [30_000], () => new NothingHappened("no")],
+  ["two snoozes", "has died", [12_000, 18_000], () => new FailedForGood("no")],
+])("nor does the run after %s and a restart, if a second record of its task %s", (_, __, snoozesMs, error) => {
   const definition = () => ({ retry: { attempts: 2, delaysMs: [600_000] } });
   withDocuments({ definition }, async (documents) => {
     const { cell } = documents;
     const id = generateId(FIRST_TOPIC);
     const steps = severalSteps(documents, error);
+    const snoozes = snoozesMs.map((ms) => new Snooze(ms));
     documents.handler = (task) => {
       if (task.payload === 0) return Bun.sleep(15_000);
-      return documents.runs.length === 1 ? Promise.reject(new Snooze(30_000)) : steps(task);
+      return task.payload === 1 && snoozes.length > 0 ? Promise.reject(snoozes.shift()) : steps(task);
     };
     // With another payload, the second record does not wait for the snooze.
     for (const payload of [1, 2]) cell.produce(0, id, payload, { key: "doc" });
