@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { runtimeOptions } from "../../../src/node/lifecycle/node.ts";
 import { type RunningNode, startRuntime } from "../../../src/node/lifecycle/running-node.ts";
+import type { TaskDefinition } from "../../../src/tasks/definition/define.ts";
 import { LaterReads } from "../../support/later-reads.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
@@ -58,6 +59,24 @@ test.concurrent("a task fails in `.later`, and is dead in the end: the log shows
   const log = JSON.stringify(cell.logged);
   expect(log).toMatch(/orders\.later:[1-3]:\d/);
   expect(log).not.toMatch(/orders[:/#]327\d\d|"partition":"?327\d\d/);
+});
+
+test.concurrent("a task without an id is in doubt, after many with one: its retry is no conflict", async () => {
+  const SLOTS = 1_024; // a partition's ring, so the last task gets the slot of the first
+  await using cell = await EmbeddedCell.open();
+  const withIds = Array.from({ length: SLOTS }, (_, i) => ({ value: String(i), headers: { "task-id": `t-${i}` } }));
+  await cell.produce("orders", withIds);
+  const execute: TaskDefinition["execute"] = ({ payload }, { attempt }) => {
+    if (payload === "no id" && attempt === 1) throw new Error("no answer");
+  };
+  const check: TaskDefinition["check"] = ({ payload }) => (payload === "no id" ? "not-executed" : "executed");
+  const retry = { attempts: 2, delaysMs: [1_000] }; // long enough to move before the check
+  const node = await cell.start(tasksOf({ execute, check, retry, onError: undefined, effectSettleMs: 0 }), OPTIONS);
+  await waitUntil("the commit", async () => (await cell.offsets("orders"))[0]?.committed === SLOTS, WAIT_MS);
+  await cell.produce("orders", [{ value: '"no id"' }]);
+  const counters = () => node.status()!.core.counters;
+  await waitUntil("its end", () => counters().executed + counters().parked > SLOTS, WAIT_MS);
+  expect(counters()).toMatchObject({ executed: SLOTS + 1, parked: 0 });
 });
 
 test.concurrent("at rest no partition has a lag, and a new owner still finds the waiting tasks [long]", async () => {
