@@ -26,3 +26,20 @@ test("a final task keeps its state", () => {
     expect(() => partition.set(10, state)).toThrow("cannot");
   expect(partition.stateOf(10)).toBe(LocalTaskState.executed);
 });
+
+test("a record that gets a used slot has nothing of the slot's last record", () => {
+  const partition = new PartitionState(3, 1, 1, { position: 0 });
+  const slots = partition.states.length;
+  partition.fetchedTo(1);
+  partition.add(0, 1, 2, "order-1", 5, 6);
+  partition.set(0, LocalTaskState.asked);
+  partition.grant(0, 7, 8);
+  partition.start(0, 8, false);
+  partition.finish(0, LocalTaskState.executed);
+  partition.skipTo(slots);
+  partition.fetchedTo(slots + 1);
+  partition.add(slots, 3, 4, null, 0, 0);
+  expect(partition.slot(slots)).toBe(0);
+  expect(partition.taskAt(slots)).toMatchObject({ id: null, payloadHi: 0, payloadLo: 0 });
+  expect([partition.grantNumberOf(slots), partition.leaseGenerations[0]]).toEqual([0, 0]);
+});
