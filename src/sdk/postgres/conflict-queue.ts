@@ -15,21 +15,17 @@ const EXCLUSIVE_MS = 1_000;
 const TASKS_MAX = 20_000;
 
 export class ConflictQueue {
-  readonly #waitMs: number;
   /** By the task's reference: how many of its runs in a row have lost a conflict. */
   readonly #conflicts = new Map<string, number>();
   /** Resolves when the next queued task may begin. */
   #free: Promise<unknown> = Promise.resolve();
 
-  constructor(waitMs: number) {
-    this.#waitMs = waitMs;
-  }
-
-  async run<T>(reference: string, signal: AbortSignal, transaction: () => Promise<T>): Promise<T> {
+  /** A queued task begins after `waitMs` at the latest. */
+  async run<T>(reference: string, signal: AbortSignal, waitMs: number, transaction: () => Promise<T>): Promise<T> {
     const conflicts = this.#conflicts.get(reference) ?? 0;
     this.#conflicts.delete(reference);
     try {
-      return await (conflicts < CONFLICTS_MIN ? transaction() : this.#enqueue(signal, transaction));
+      return await (conflicts < CONFLICTS_MIN ? transaction() : this.#enqueue(signal, waitMs, transaction));
     } catch (thrown) {
       if (isConflict(thrown)) this.#conflicts.set(reference, conflicts + 1);
       if (this.#conflicts.size > TASKS_MAX) this.#conflicts.delete(this.#conflicts.keys().next().value!);
@@ -37,8 +33,8 @@ export class ConflictQueue {
     }
   }
 
-  #enqueue<T>(signal: AbortSignal, transaction: () => Promise<T>): Promise<T> {
-    const began = endsWithin(this.#free, this.#waitMs);
+  #enqueue<T>(signal: AbortSignal, waitMs: number, transaction: () => Promise<T>): Promise<T> {
+    const began = endsWithin(this.#free, waitMs);
     const ended = Promise.race([began, rejectOnAbort(signal)]).then(transaction);
     this.#free = began.then(() => endsWithin(ended, EXCLUSIVE_MS));
     return ended;

@@ -12,7 +12,7 @@ import { createHandler } from "../../../src/sdk/http/index.ts";
 import { type PostgresTaskDefinition, postgresTasks, pruneTasks, TABLE_SQL } from "../../../src/sdk/postgres/index.ts";
 import { endText } from "../../../src/admin/text/task-end-text.ts";
 import { describeError } from "../../../src/util/errors.ts";
-import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
+import { resolveTasks, TASK_DEFAULTS } from "../../../src/tasks/loading/resolve.ts";
 import { runHere } from "../../cli/run-here.ts";
 import { createClient } from "../../../src/sdk/client/index.ts";
 import { EmbeddedCell, LOCAL } from "../../support/embedded-cell.ts";
@@ -54,6 +54,15 @@ test("PostgreSQL ends a transaction that is idle beyond handlerTimeoutMs, unless
   const tasks = tasksOf(() => Bun.sleep(1_200), { handlerTimeoutMs: 400 });
   expect([await run(tasks), await effects()]).toEqual([expect.any(Error), []]);
   expect([await run(tasks, { isDebugged: true }), await effects()]).toEqual([null, ["t-1"]]);
+});
+
+test("the node's time limit is the transaction's, if the definition has none", async () => {
+  await using cell = await EmbeddedCell.open();
+  const limit = Promise.withResolvers<unknown>();
+  const exported = tasksOf(async (_, tx) => limit.resolve(await tx.query("SHOW idle_in_transaction_session_timeout")));
+  await cell.produce("orders", [{ value: "{}", headers: { "task-id": "t-1" } }]);
+  await cell.start(resolveTasks([{ name: "test", exported }], { ...TASK_DEFAULTS, handlerTimeoutMs: 600_000 }));
+  expect(await limit.promise).toMatchObject({ rows: [{ idle_in_transaction_session_timeout: "10min" }] });
 });
 
 test.each<[string, Definition["execute"]]>([
