@@ -101,7 +101,7 @@ spec:
             - { name: KAFKA_CA_FILE, value: /secrets/kafka/ca.crt }
             - { name: KAFKA_CERT_FILE, value: /secrets/kafka/tls.crt }
             - { name: KAFKA_KEY_FILE, value: /secrets/kafka/tls.key }
-            # One certificate for all pods, with the name of the Service vouch-http. It needs no pod's address.
+            # CHANGE: one certificate for all pods, with the name of the Service vouch-http. It needs no pod's address.
             # For plain HTTP, delete these three and the scheme of the probes. Rename the Services' `https` to `http`.
             - { name: VOUCH_HTTP_CA_FILE, value: /secrets/http/ca.crt }
             - { name: VOUCH_HTTP_CERT_FILE, value: /secrets/http/tls.crt }

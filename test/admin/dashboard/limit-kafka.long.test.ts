@@ -4,7 +4,7 @@ import { NARROW, openBrowser, Tab, WIDE } from "./browser.ts";
 import { openShop, send, tasksOf } from "./shop.ts";
 
 const PER_SECOND = 10;
-/** docs/tasks/ordering.md: one burst for the leader, and one for each of three nodes. */
+/** docs/reference/limits.md: one burst for the leader, and one for each of three nodes. */
 const BURSTS = 4 * (1 + PER_SECOND / 5);
 const TASKS = 6_000;
 

@@ -56,7 +56,7 @@ test.each(RUNTIMES)(
     expect(report).toMatchObject({ "entries booked": 1_000, "booked twice": 0, "out of order": 0 });
     expect(report["refused for a moment"]).toBeGreaterThan(0);
     expect(report["most at once"]).toBeLessThanOrEqual(8);
-    // The worst cases of docs/tasks/ordering.md, and the requests that began in the second before.
+    // The worst cases of docs/reference/limits.md, and the requests that began in the second before.
     expect(report["most in a second"]).toBeLessThanOrEqual(100 + 4 * 21 + 8);
     expect(report["most in a second for one account"]).toBeLessThanOrEqual(23 + 1);
   },

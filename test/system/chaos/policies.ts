@@ -115,7 +115,7 @@ export class PolicyJudge {
       outOfOrder: tasksOf(accounts.flatMap(overtaken)),
       besideItsKey: tasksOf(accounts.flatMap((runs) => tooMany(runs, 1))),
       overConcurrency: tasksOf(tooMany(limited, concurrency)),
-      // The burst is the worst case of docs/tasks/ordering.md, "How exact the rate is".
+      // The burst is the worst case of docs/reference/limits.md, "How exact the rate is".
       overRate: tasksOf(tooFast(limited, perSecond, (policies.nodes + 1) * (1 + perSecond / 5))),
       overKeyConcurrency: tasksOf(
         groups(limited, ({ key }) => key).flatMap((runs) => tooMany(runs, perKey.concurrency)),

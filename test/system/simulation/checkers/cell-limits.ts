@@ -13,7 +13,7 @@ import { zombiesOf } from "./zombies.ts";
 type Start = HistoryEventOf<"handler-start" | "check-start" | "sample-start">;
 
 /**
- * The burst that docs/tasks/ordering.md allows beyond the rate: the leader and each node may have saved the tokens
+ * The burst that docs/reference/limits.md allows beyond the rate: the leader and each node may have saved the tokens
  * of a fifth of a second.
  */
 function burstOf(perSecond: number, nodes: number, burst = 1): number {
