@@ -26,7 +26,6 @@ const { values } = parseArgs({
     remember: { type: "string" }, // a small dedup window, such as 100
     compiled: { type: "boolean", default: false }, // the nodes are machine code, with their handlers compiled in
     nodejs: { type: "boolean", default: false }, // one of the three nodes runs on Node.js
-    "default-times": { type: "boolean", default: false }, // instead of the shorter `NODE_TIMING`
     json: { type: "boolean", default: false },
     keep: { type: "boolean", default: false },
   },
@@ -41,7 +40,7 @@ if (!(rate > 0 && Number.isFinite(rate))) refuse(`--rate: expected a number abov
 const remember = values.remember === undefined ? undefined : Number(values.remember);
 if (remember !== undefined && !(Number.isSafeInteger(remember) && remember > 0))
   refuse(`--remember: expected a whole number above 0, got ${values.remember}`);
-const { coordinator, nodejs, "default-times": defaultTimes } = values;
+const { coordinator, nodejs } = values;
 if (coordinator !== "zookeeper" && coordinator !== "kafka")
   refuse(`--coordinator: expected zookeeper or kafka, got ${coordinator}`);
 const kinds = Object.keys(FAULTS[coordinator]);
@@ -51,7 +50,7 @@ for (const name of given?.flat() ?? [])
 const plan = given ?? drawPlan(FAULTS[coordinator], minutes, new Random(seed).split("plan"));
 await using _compiled = values.compiled ? await compileNodes([join(import.meta.dir, "task-module.ts")]) : null;
 const folder = mkdtempSync(join(tmpdir(), "vouch-chaos-"));
-const run = new ChaosRun(folder, { seed, rate, coordinator, remember, nodejs, defaultTimes });
+const run = new ChaosRun(folder, { seed, rate, coordinator, remember, nodejs });
 run.say(`files are in ${folder}; the plan is ${plan.map((step) => step.join("+")).join()}`);
 const verdict = await run.carryOut(plan, minutes * 60_000);
 const clean = verdict.clean && run.troubles.length === 0;

@@ -33,8 +33,6 @@ export interface ClusterOptions {
   readonly remember: number | undefined;
   /** The last of `NODES` runs on Node.js. */
   readonly nodejs: boolean;
-  /** The nodes get the default times instead of `NODE_TIMING`. */
-  readonly defaultTimes: boolean;
 }
 
 export class ChaosCluster implements AsyncDisposable {
@@ -47,7 +45,6 @@ export class ChaosCluster implements AsyncDisposable {
   readonly #coordinator: CoordinatorKind;
   readonly #remember: number | undefined;
   readonly #nodejs: boolean;
-  readonly #defaultTimes: boolean;
   readonly #stack = new AsyncDisposableStack();
   /** The addresses of the proxies, by service and node. */
   readonly #addresses = new Map<string, string[]>();
@@ -56,9 +53,8 @@ export class ChaosCluster implements AsyncDisposable {
   #refusingUrl = "";
   #secrets: readonly string[] = [];
 
-  constructor(folder: string, { coordinator, remember, nodejs, defaultTimes }: ClusterOptions) {
+  constructor(folder: string, { coordinator, remember, nodejs }: ClusterOptions) {
     this.#nodejs = nodejs;
-    this.#defaultTimes = defaultTimes;
     this.#coordinator = coordinator;
     this.#remember = remember;
     this.#folder = folder;
@@ -110,7 +106,7 @@ export class ChaosCluster implements AsyncDisposable {
     });
     await this.network.proxy({ service: "peers", host: PEER_HOST, port: peerPort, target: peerPort, ends });
     const options = {
-      ...(this.#defaultTimes ? {} : NODE_TIMING),
+      ...NODE_TIMING,
       ...(this.#remember === undefined ? {} : { remember: this.#remember }),
       nodeId: name,
       advertiseHost: PEER_HOST,
