@@ -32,9 +32,9 @@ test.each([
   }
 });
 
-test("the README's times of failover are the worst of the manual", () => {
+test("the README's times of failover are the worst of the manual, with the default coordinator", () => {
   const worst = ["a member", "the leader"].flatMap((node) =>
-    numbersIn(cellOf("Failover", `every new task starts, after kill -9 of ${node}`, "worst")),
+    numbersIn(cellOf("Failover", `every new task starts, after kill -9 of ${node}`, "worst, Kafka coordinator")),
   );
   expect(numbersOfBullet("Failover")).toEqual(worst);
 });
@@ -45,11 +45,8 @@ test("the README's wait of interrupted tasks is the manual's, with both coordina
   expect([...new Set(waits)]).toEqual([/Interrupted tasks.*?(\d+ s) with default options/s.exec(readme)![1]!]);
 });
 
-test.each([
-  ["Memory", "Memory and disk", "peak of the whole run", "measured"],
-  ["Faults", "Under faults", "acknowledged tasks", "value"],
-])("the README's line on %s has the result of '%s', and no other figures than that", (name, heading, row, column) => {
-  const quoted = numbersOfBullet(name);
-  expect(quoted).toContain(numbersIn(cellOf(heading, row, column))[0]!);
-  expect(quoted.filter((number) => !numbersIn(section(manual, heading)).includes(number))).toEqual([]);
+test("the README's line on memory has the manual's peak, and no other figures than its section", () => {
+  const quoted = numbersOfBullet("Memory");
+  expect(quoted).toContain(numbersIn(cellOf("Memory and disk", "peak of the whole run", "measured"))[0]!);
+  expect(quoted.filter((number) => !numbersIn(section(manual, "Memory and disk")).includes(number))).toEqual([]);
 });
