@@ -10454,17 +10454,13 @@ var init_errors2 = __esm(() => {
 
 // src/sdk/postgres/conflict-queue.ts
 class ConflictQueue {
-  #waitMs;
   #conflicts = new Map;
   #free = Promise.resolve();
-  constructor(waitMs) {
-    this.#waitMs = waitMs;
-  }
-  async run(reference, signal, transaction) {
+  async run(reference, signal, waitMs, transaction) {
     const conflicts = this.#conflicts.get(reference) ?? 0;
     this.#conflicts.delete(reference);
     try {
-      return await (conflicts < CONFLICTS_MIN ? transaction() : this.#enqueue(signal, transaction));
+      return await (conflicts < CONFLICTS_MIN ? transaction() : this.#enqueue(signal, waitMs, transaction));
     } catch (thrown) {
       if (isConflict(thrown))
         this.#conflicts.set(reference, conflicts + 1);
@@ -10473,8 +10469,8 @@ class ConflictQueue {
       throw thrown;
     }
   }
-  #enqueue(signal, transaction) {
-    const began = endsWithin(this.#free, this.#waitMs);
+  #enqueue(signal, waitMs, transaction) {
+    const began = endsWithin(this.#free, waitMs);
     const ended = Promise.race([began, rejectOnAbort(signal)]).then(transaction);
     this.#free = began.then(() => endsWithin(ended, EXCLUSIVE_MS));
     return ended;
@@ -11876,13 +11872,16 @@ function postgresTasks(definition) {
       return [name, reference];
     throw new NothingHappened(NO_GROUP, { retryAfterMs: 0 });
   };
-  const idleMs = rest.handlerTimeoutMs ?? TASK_DEFAULTS.handlerTimeoutMs;
-  const settings = ({ isDebugged }) => `SET LOCAL idle_in_transaction_session_timeout = ${isDebugged ? 0 : idleMs}; ${WATCH_CLIENT}; ${PROBE_CLIENT}`;
+  const limitMs = ({ handlerTimeoutMs = Infinity }) => Number.isFinite(handlerTimeoutMs) ? handlerTimeoutMs : rest.handlerTimeoutMs ?? TASK_DEFAULTS.handlerTimeoutMs;
+  const settings = (context) => {
+    const idleMs = context.isDebugged ? 0 : limitMs(context);
+    return `SET LOCAL idle_in_transaction_session_timeout = ${idleMs}; ${WATCH_CLIENT}; ${PROBE_CLIENT}`;
+  };
   const begin = `BEGIN${isolation === undefined ? "" : ` ISOLATION LEVEL ${isolation}`}`;
   const beginCheck = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${CHECK_LOCK_MS}`;
-  const waitMs = Math.ceil(idleMs / 4);
-  const queue = new ConflictQueue(waitMs);
-  const transact = (task, context) => withConnection(poolOf(context), context.signal, waitMs, async (client) => {
+  const waitMs = (context) => Math.ceil(limitMs(context) / 4);
+  const queue = new ConflictQueue;
+  const transact = (task, context) => withConnection(poolOf(context), context.signal, waitMs(context), async (client) => {
     if (await insertRow(client, `${begin}; ${settings(context)}`, buildRowKey(task, context))) {
       const hooks = new EnqueuedFollowUps(context.linkFollowUp);
       await commitAfter(client, { signal: context.signal, isolation, hooks }, (tx) => runHandler(definition, task, tx, context));
@@ -11898,8 +11897,8 @@ function postgresTasks(definition) {
     [APP_VIOLATION]: poolCheck(pool),
     onUnknown: rest.onUnknown ?? "execute",
     effectSettleMs: rest.effectSettleMs ?? 0,
-    execute: (task, context) => queue.run(task.reference, context.signal, () => transact(task, context)),
-    check: (task, context) => withConnection(poolOf(context), context.signal, waitMs, async (client) => {
+    execute: (task, context) => queue.run(task.reference, context.signal, waitMs(context), () => transact(task, context)),
+    check: (task, context) => withConnection(poolOf(context), context.signal, waitMs(context), async (client) => {
       const isNew = await insertRow(client, `${beginCheck}; ${settings(context)}`, buildRowKey(task, context));
       await client.query("ROLLBACK");
       return isNew ? "not-executed" : "executed";
